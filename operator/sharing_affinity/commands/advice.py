@@ -4,18 +4,22 @@
 """
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.findings import Finding
 from sharing_affinity.api.parsing.json_types import JSON
 from sharing_affinity.api.shell_words import word
+from sharing_affinity.commands.drain.planning import DrainPlanner
 from sharing_affinity.engine import Engine, PodKey
 from sharing_affinity.engine.features.drains import Drain
 from sharing_affinity.engine.features.node_groups.scale_up import NewNode
+from sharing_affinity.engine.features.rebalancing.scope import Scope
 from sharing_affinity.engine.reports.models import model_names
 from sharing_affinity.engine.reports.waiting import Category, Refused
 from sharing_affinity.simulator.preemption import pod_fields
+from sharing_affinity.simulator.simulation import Simulation
 
 
 def shortages(refused: Iterable[Refused]) -> list[Refused]:
@@ -32,22 +36,40 @@ def uncordons(refused: Sequence[Refused]) -> list[JSON]:
     return [{"for": pods, "reason": str(cordon), "advice": cordon.advice} for cordon, pods in waiting.items()]
 
 
-def drain_fields(engine: Engine, drain: Drain) -> JSON:
+def drains_fields(simulation: Simulation, drains: Sequence[Drain]) -> dict[DeviceId, JSON]:
+    """Describe the drains of one plan, by device. Call this in the state before the first drain."""
+    moved = _starting_first(simulation, drains) if drains and not simulation.outage else ()
+    return {drain.device.id: _drain_fields(simulation.engine, drain, moved) for drain in drains}
+
+
+def _starting_first(simulation: Simulation, drains: Sequence[Drain]) -> set[PodKey]:
+    """Ask the planner of ``drain`` for the pods that it would move without downtime."""
+    cordoned, pods = {drain.device.id for drain in drains}, simulation.engine.reports.pods
+    leaving = {move.pod: pods[move.pod] for drain in drains for move in drain.moves}
+    forecasts = DrainPlanner(simulation, Scope(must_leave=True), cordoned.__contains__).plan(
+        leaving.values(), {}
+    )
+    return {one.move.pod.key for one in forecasts.values() if one.move}
+
+
+def _drain_fields(engine: Engine, drain: Drain, moved: Container[PodKey]) -> JSON:
     driver, pool, device = drain.device.id
     return {
         "pool": pool,
         "device": device,
         "lock": dict(drain.device.occupancy.keys),
-        "pods": [_evicted(engine, move.pod, move.node) for move in drain.moves],
+        "pods": [_leaving(engine, move.pod, move.node, moved) for move in drain.moves],
         "for": [pod_fields(key) for key in drain.served],
         "command": f"sharing-affinity drain device {word(pool)}/{word(device)} --driver {word(driver)}",
     }
 
 
-def _evicted(engine: Engine, key: PodKey, node: str) -> JSON:
+def _leaving(engine: Engine, key: PodKey, node: str, moved: Container[PodKey]) -> JSON:
     fields = {**pod_fields(key), "newNode": node}
     if engine.reports.pods[key].ends_by_itself:
         fields["losesWork"] = True
+    if key in moved:
+        fields["startsFirst"] = True
     return fields
 
 

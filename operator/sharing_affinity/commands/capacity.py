@@ -1,9 +1,10 @@
 """The answer of ``sharing-affinity capacity`` as data. `docs/schemas/capacity.schema.json` has the fields."""
 
 from collections import Counter
-from collections.abc import Container, Iterable, Iterator, Sequence
-from typing import Final
+from collections.abc import Collection, Container, Iterable, Iterator, Sequence
+from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.api.findings import Actor, Cause, Variant
@@ -15,7 +16,7 @@ from sharing_affinity.commands.explain.staying_pods import StayingPods
 from sharing_affinity.commands.rebalance.remedy import Remedies, Remedy
 from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.evaluations import at_once
-from sharing_affinity.engine.features.drains import Drain, DrainSearch
+from sharing_affinity.engine.features.drains import Drain, Drains, DrainSearch
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
 from sharing_affinity.engine.relocation import loose_among
 from sharing_affinity.engine.reports.capacity import (
@@ -51,12 +52,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     shortages = advice.shortages(groups)
     unserved = by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
     refused = [(one.group.driver, pod) for one in groups if not one.is_served for pod in one.pods]
-    # Nodes and drains are only for the pods that still wait after `rebalance`.
-    with engine.handle.scenario() as world:
-        remedy = Remedies(simulation).best(world) if refused else None
-        unserved = [pod for pod in unserved if not (remedy and pod.key in remedy.served)]
-        plan = at_once(engine.node_planner.plan(now))
-        search = DrainSearch(engine.handle, now, repacking=False).run_for(unserved)
+    remedy, plan, search, drains = _best_steps(simulation, unserved, rebalances=bool(refused))
     served = Counter(plan.served.values())
     repacking = DrainSearch(engine.handle, now, repacking=True).run()
     names = (
@@ -67,7 +63,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
     drivers, staying = [], StayingPods(simulation)
     for name in sorted(names, key=lambda name: (not name, name)):
         own = [device for device in devices if device.id[0] == name]
-        emptied, drains = ([d for d in one.drains if d.device.id[0] == name] for one in (repacking, search))
+        emptied = [drain for drain in repacking.drains if drain.device.id[0] == name]
         spare = _spare(simulation, own, emptied)
         spreads = any(pool.spreads for pool in engine.reports.pools_of(name))
         if spreads and not any(group.driver == name for group in waiting):
@@ -92,7 +88,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                     "pods": served[name],
                     **_kinds(simulation, plan, name),
                 },
-                "drains": [advice.drain_fields(engine, drain) for drain in drains],
+                "drains": [fields for device, fields in drains.items() if device[0] == name],
                 **spare,
                 "repacking": _won(len(emptied), sum(len(drain.moves) for drain in emptied)),
             }
@@ -113,6 +109,50 @@ def devices_only(simulation: Simulation, devices: Sequence[DeviceUse], namespace
         troubles = _unusable(simulation, own) | _never_started(simulation, own, namespace)
         drivers.append({"driver": name, **_devices(own), **troubles, **empty})
     return {"drivers": drivers, "fittingPods": 0, "drainsComplete": False, "devicesOnly": True}
+
+
+class _Steps(NamedTuple):
+    """A run of ``rebalance``, and the nodes or drains for the pods that still wait after that run."""
+
+    remedy: Remedy | None
+    scale_up: ScaleUp
+    search: Drains
+    drains: dict[DeviceId, JSON]
+
+    def count_served(self) -> int:
+        by_drains = {key for drain in self.search.drains for key in drain.served}
+        return len(by_drains.union(self.remedy.served if self.remedy else ()))
+
+
+def _best_steps(simulation: Simulation, waiting: Sequence[Pod], *, rebalances: bool) -> _Steps:
+    """Plan the steps so that no pod restarts twice: ``rebalance`` uses no device that is drained afterwards.
+
+    The reader cordons these devices first. If that serves fewer pods, other devices are drained instead.
+    """
+    first = _steps(simulation, waiting, Remedies(simulation) if rebalances else None)
+    if first.remedy is None or not (contested := first.remedy.devices.intersection(first.drains)):
+        return first
+    second = _steps(simulation, waiting, Remedies(simulation, first.drains), spares=True)
+    valid = [second] if contested.issubset(second.drains) else []
+    if not valid or second.count_served() < first.count_served():
+        valid.append(_steps(simulation, waiting, Remedies(simulation), spares=True))
+    return max(valid, key=_Steps.count_served)
+
+
+def _steps(
+    simulation: Simulation, waiting: Sequence[Pod], remedies: Remedies | None, *, spares: bool = False
+) -> _Steps:
+    """Plan the steps once. With ``spares``, no device is drained that ``rebalance`` uses."""
+    engine, now = simulation.engine, simulation.now
+    with engine.handle.scenario() as world:
+        remedy = remedies.best(world) if remedies else None
+        if remedy is not None and not remedy.served:
+            remedy = None
+        waiting = [pod for pod in waiting if not (remedy and pod.key in remedy.served)]
+        scale_up = at_once(engine.node_planner.plan(now))
+        spared: Collection[DeviceId] = remedy.devices if remedy and spares else ()
+        search = DrainSearch(engine.handle, now, repacking=False).run_for(waiting, spared)
+        return _Steps(remedy, scale_up, search, advice.drains_fields(simulation, search.drains))
 
 
 def _served_by_operator(shortages: Iterable[Refused]) -> JSON:

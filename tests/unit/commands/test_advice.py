@@ -6,6 +6,8 @@ from harness.builders import running
 from harness.builders.running import LABEL, TIER, find
 from harness.cli.commands import Cli
 
+from sharing_affinity.api.dra.cordons import DeviceName, cordon_of
+from sharing_affinity.api.names import RESOURCE_API_VERSION
 from sharing_affinity.cli._cluster._live import of_objects
 from sharing_affinity.commands import capacity
 from sharing_affinity.engine import Options
@@ -167,6 +169,54 @@ def test_block_of_drain_commands_has_no_comment_and_no_value(cli):
         for metadata in (raw["metadata"], raw["spec"].get("template", {}).get("metadata", {})):
             metadata.get("labels", {}).pop(LABEL, None)
     text = cli.run("capacity", "-f", cli.file(*objects, *waiter("w")))[1]
-    before, _, after = text.partition("in this order, then uncordon the devices:\n")
+    before, _, after = text.partition("in this order:\n")
     assert "n0/gpu0 (tier=$(id)) for default/w" in before
-    assert after.partition("\n\n")[0] == f"  sharing-affinity drain device n0/gpu0 --driver {o.DRIVER}"
+    assert after.partition("\n\n")[0].splitlines() == [
+        f"  sharing-affinity {verb} device n0/gpu0 --driver {o.DRIVER}" for verb in ("drain", "uncordon")
+    ]
+
+
+def commands(cli, *objects):
+    """The block of commands that `capacity` prints, each as its verb and its device."""
+    text = cli.run("capacity", "-f", cli.file(*objects))[1]
+    lines = [line.split() for line in text.partition("in this order:\n")[2].partition("\n\n")[0].splitlines()]
+    return [" ".join(words[1:2] + words[3:4]) for words in lines]
+
+
+def test_all_devices_are_cordoned_first_and_each_is_uncordoned_once_it_is_empty(cli):
+    objects = [*dump("A", "B", "CC", keys=[TIER]), *waiter("v", "one"), *waiter("w", "two")]
+    assert commands(cli, *objects) == [
+        "cordon n0/gpu0",
+        "cordon n0/gpu2",
+        "drain n0/gpu0",
+        "uncordon n0/gpu0",
+        "drain n0/gpu2",
+        "uncordon n0/gpu2",
+    ]
+
+
+def test_devices_for_one_pod_stay_cordoned_until_all_are_empty(cli):
+    objects = [*dump("A", "B", "CC", keys=[TIER]), *waiter("w", request={"count": 2})]
+    verbs = [command.split()[0] for command in commands(cli, *objects)]
+    assert verbs == ["cordon", "cordon", "drain", "drain", "uncordon", "uncordon"]
+
+
+def test_pod_that_a_drain_moves_without_downtime_is_not_listed_as_evicted(cli):
+    objects = [*running.dump("AS", "TT", keys=[TIER], kinds=dict.fromkeys("ST", "StatefulSet")), *waiter("w")]
+    text = " ".join(cli.run("capacity", "-f", cli.file(*objects))[1].split())
+    assert "moves 1 pod(s) without downtime: default/online-a-0; evicts 1 pod(s): default/online-s-0 " in text
+    assert [pod.get("startsFirst") for pod in report(cli, *objects)["drains"][0]["pods"]] == [True, None]
+
+
+def test_rebalance_puts_no_pod_on_a_device_that_is_drained_next(cli):
+    gpus, kinds = ("A", "SS", "J", "K"), {"S": "StatefulSet", "J": "Job", "K": "Job"}
+    objects = [*running.dump(*gpus, keys=[TIER], kinds=kinds), *waiter("v", "one"), *waiter("w", "two")]
+    driver = report(cli, *objects)
+    (drain,) = driver["drains"]
+    assert [pod["name"] for pod in drain["pods"]] == ["online-s-0", "online-s-1"]
+    assert commands(cli, *objects) == ["cordon n0/gpu1", "rebalance", "drain n0/gpu1", "uncordon n0/gpu1"]
+
+    rule = cordon_of(DeviceName(o.DRIVER, "n0", "gpu1"), RESOURCE_API_VERSION) | {"metadata": o.meta("rule")}
+    flags = driver["rebalance"]["command"].split()[2:]
+    plan = cli.answer("rebalance", "--dry-run", "-f", cli.file(*objects, rule), *flags, warning="--max-moves")
+    assert [pod["name"] for pod in plan["served"]] == ["v"]

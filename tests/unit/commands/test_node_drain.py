@@ -155,7 +155,8 @@ def test_pods_of_manifests_are_started_before_the_drain(cli):
 def test_table_has_the_verdict_first_and_the_remedies_last(cli):
     _, out, _ = cli.run("explain", "no", "n0", "-f", cli.file(*cluster("AA", "b", "cc"), budget()))
     assert out.startswith("A drain of node n0 would not finish. Of 2 pod(s), 1 would wait, 1 could not be")
-    assert out.endswith(f"sharing-affinity drain device n1/gpu0 --driver {o.DRIVER}\n\n")
+    device = f"device n1/gpu0 --driver {o.DRIVER}"
+    assert out.endswith(f"  sharing-affinity drain {device}\n  sharing-affinity uncordon {device}\n\n")
 
 
 def test_unknown_node_and_invalid_budget_are_bad_input(cli):

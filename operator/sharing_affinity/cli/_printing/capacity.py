@@ -45,9 +45,7 @@ def show(content: ReadOnlyJSON, *, wide: bool) -> None:
             print(f"Repacking could free {could['devices']} device(s) by moving {could['moves']} pod(s).\n")
         if wide or not driver["waiting"]:
             _show_spare(driver.get("spare", ()), wide)
-        if driver["drains"] and "rebalance" in driver:
-            print("These drains assume that `rebalance` has run.")
-        advice.show_drains(driver["drains"], wide)
+        advice.show_drains(driver["drains"], wide, rebalance=driver.get("rebalance", {}).get("command", ""))
     if won := content.get("repacked"):
         freed = f"{won['devices']} device(s) by {won['moves']} move(s)"
         print(f"Since the operator last started or failed over, repacking has freed {freed}.")
@@ -177,7 +175,7 @@ def _show_waiting(driver: ReadOnlyJSON, wide: bool) -> None:
     advice.show_stays(driver.get("stays", ()))
     advice.show_cordons(driver.get("cordons", ()), wide)
     if "rebalance" in driver:
-        advice.show_rebalance(driver["rebalance"], wide)
+        advice.show_rebalance(driver["rebalance"], wide, has_drains=bool(driver["drains"]))
     if kinds := driver["scaleUp"].get("kinds"):
         advice.show_node_kinds(kinds)
     elif nodes := driver["scaleUp"]["nodes"]:

@@ -51,7 +51,7 @@ def show(content: ReadOnlyJSON, *, wide: bool) -> None:
     advice.show_node_kinds(content["newNodes"])
     if content["drains"]:
         print(f"Without a new node, run `kubectl cordon {word(node)}` and free devices before you drain it.")
-        advice.show_drains(content["drains"], wide)
+        advice.show_drains(content["drains"], wide, pods_wait=False)
     if counts["Pending"] and not (content["newNodes"] or content["drains"]):
         print("To make room, add a node that fits the Pending pods, or scale down other workloads.")
     others = (one for one in evictions if (one["namespace"], one["name"]) not in saved)

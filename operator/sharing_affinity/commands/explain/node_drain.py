@@ -294,7 +294,7 @@ class _NodeDrain:
         needed = {new.origin for new in plan.new_nodes if not waiting.isdisjoint(new.pods)}
         nodes = [new for new in plan.new_nodes if new.origin in needed]
         return {
-            "drains": [advice.drain_fields(engine, drain) for drain in drains],
+            "drains": list(advice.drains_fields(self._simulation, drains).values()),
             "newNodes": advice.node_kinds(engine, nodes),
         }
 

@@ -4,10 +4,12 @@ It asks the planner of ``rebalance``: first without flags, and then with ``--del
 serves waiting pods first. So ``--max-moves`` keeps it from also spreading other pods.
 """
 
+from collections.abc import Collection
 from functools import cached_property
 from math import inf
 from typing import Final, NamedTuple
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.commands.cluster import partial_view
 from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.features.moves.side_by_side import Relief
@@ -24,13 +26,15 @@ MUST_SEE: Final = frozenset({"Node", "PodDisruptionBudget", "Service", partial_v
 class Remedy(NamedTuple):
     """A run of ``rebalance``, with the pods that it serves and the moves that it begins for them.
 
-    ``open_moves`` is the number of unfinished moves, which each run finishes first.
+    ``open_moves`` is the number of unfinished moves, which each run finishes first. ``devices`` are those
+    that its pods leave or get.
     """
 
     deletes_empty_dirs: bool
     served: frozenset[PodKey]
     moves: int
     open_moves: int
+    devices: frozenset[DeviceId]
 
     @property
     def total_moves(self) -> int:
@@ -43,10 +47,13 @@ class Remedy(NamedTuple):
 
 
 class Remedies:
-    """Plans each run only when it is first needed. The simulation must not change meanwhile."""
+    """Plans each run only when it is first needed. The simulation must not change meanwhile.
 
-    def __init__(self, simulation: Simulation) -> None:
-        self._simulation = simulation
+    ``cordoned`` are the devices that the reader is told to cordon before the run.
+    """
+
+    def __init__(self, simulation: Simulation, cordoned: Collection[DeviceId] = ()) -> None:
+        self._simulation, self._cordoned = simulation, cordoned
 
     def for_pod(self, key: PodKey) -> Remedy | None:
         """Return the run with the fewest flags that serves a pod, or None."""
@@ -81,8 +88,9 @@ class Remedies:
         served = [*relief.fitting, *relief.served] if open_moves else relief.served
         # Without its Event, the move that has failed may be among these.
         doubtful = () if self._simulation.failed_moves else self._simulation.after_failed_move
+        devices = frozenset(one for move in relief.moves for one in (*move.source, *move.destination.devices))
         return Remedy(
-            deletes_empty_dirs, frozenset(served).difference(doubtful), len(relief.moves), open_moves
+            deletes_empty_dirs, frozenset(served).difference(doubtful), len(relief.moves), open_moves, devices
         )
 
     def _count_open_moves(self) -> int:
@@ -96,4 +104,4 @@ class Remedies:
         engine, failed = self._simulation.engine, dict(self._simulation.failed_moves)
         scope = Scope(deletes_empty_dirs=deletes_empty_dirs, failed=failed)
         candidates = Candidates(engine.handle, self._simulation.now, scope)
-        return on_demand(engine.handle, candidates).serve(world, inf)
+        return on_demand(engine.handle, candidates, self._cordoned).serve(world, inf)

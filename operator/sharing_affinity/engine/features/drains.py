@@ -40,6 +40,7 @@ from sharing_affinity.engine.features.moves.baseline import (
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.moves.destinations import Destinations
 from sharing_affinity.engine.features.moves.movers import Movers, evictable_pods, is_doomed
+from sharing_affinity.engine.features.room_planner.options import Underway
 from sharing_affinity.engine.features.room_planner.planner import RoomPlanner
 from sharing_affinity.engine.features.room_planner.policy import Option, Policy, SimulatedMove
 from sharing_affinity.engine.features.room_planner.survey import Room, Source, Survey, survey_steps
@@ -146,17 +147,17 @@ class _Repacking(Policy):
     def move_all(
         self, option: Option, waiting: Pod, closed: Collection[DeviceId], world: Scenario
     ) -> list[SimulatedMove]:
-        """Drain one device after the other, as the suggested commands do."""
+        """Cordon all devices, and drain one after the other, as the suggested commands do."""
         moves: list[SimulatedMove] = []
         for source in option.sources:
-            if any(source.id in arrival.devices for _, arrival in moves) or not (
-                more := self.drain(source, world)
-            ):
+            if not (more := self.drain(source, world, option.devices)):
                 break
             moves += more
         return moves
 
-    def drain(self, source: Source, outer: Scenario) -> list[SimulatedMove]:
+    def drain(
+        self, source: Source, outer: Scenario, cordoned: Collection[DeviceId] = ()
+    ) -> list[SimulatedMove]:
         """Simulate in ``outer`` the drain of a device. Empty: the rules or the limits do not allow it."""
         # Not the holders at the start: an earlier drain may have moved a pod with several devices.
         pods = evictable_pods(self.state, source.id)
@@ -170,7 +171,7 @@ class _Repacking(Policy):
             self.is_complete = False
             return []
         with suppress(Abort), self.state.scenario() as world:
-            moves = self._replace_all(source, pods, world)
+            moves = self._replace_all(source, pods, {*self.found, source.id, *cordoned}, world)
             self._tried += 1
             self._decisions += len(pods)
             if len(moves) < len(pods) or (jobs := self._jobs[-1].after(source, moves)).fail_a_job(self.state):
@@ -187,9 +188,11 @@ class _Repacking(Policy):
     def _may_all_leave(self, pods: Sequence[Pod]) -> bool:
         return not (self.movers.objection(pods) or any(is_doomed(self.state, pod) for pod in pods))
 
-    def _replace_all(self, source: Source, pods: Sequence[Pod], world: Scenario) -> list[SimulatedMove]:
+    def _replace_all(
+        self, source: Source, pods: Sequence[Pod], cordoned: set[DeviceId], world: Scenario
+    ) -> list[SimulatedMove]:
         """Simulate the replacements of a device's pods, up to the first that gets no place."""
-        moves = (self.move(pod, [source.id], self.found, world) for pod in pods)
+        moves = (self.move(pod, [source.id], cordoned, world) for pod in pods)
         return list(filter(None, takewhile(bool, moves)))
 
 
@@ -229,9 +232,11 @@ class _Draining(_Repacking):
         return not any(all(user.key in leaving for user in state.live_pods(claim)) for claim in named)
 
     @override
-    def _replace_all(self, source: Source, pods: Sequence[Pod], world: Scenario) -> list[SimulatedMove]:
+    def _replace_all(
+        self, source: Source, pods: Sequence[Pod], cordoned: set[DeviceId], world: Scenario
+    ) -> list[SimulatedMove]:
         """Stop also at a pod that gets a worse place, or if no fewer devices would be locked."""
-        state, cordoned, moves = self.state, {*self.found, source.id}, []
+        state, moves = self.state, []
         replacements = [
             (pod, Destinations(state, self.movers.mover(pod), redundancy_of(state, pod), self.movers.now))
             for pod in pods
@@ -274,11 +279,14 @@ class DrainSearch:
                     targets.update({*arrival.devices for _, arrival in moves})
             return Drains(tuple(policy.found.values()), policy.is_complete)
 
-    def run_for(self, waiting: Sequence[Pod]) -> Drains:
-        """Find the least harmful drains that these pending pods need. The most important pod comes first."""
+    def run_for(self, waiting: Sequence[Pod], spared: Collection[DeviceId] = ()) -> Drains:
+        """Find the least harmful drains that these pending pods need. The most important pod comes first.
+
+        The ``spared`` devices are not drained.
+        """
         policy, hopeless = self._policy, set[Hashable]()
         sources = sorted(self._sources() if waiting else (), key=lambda one: (self._harm(one), one.id))
-        planner = RoomPlanner(policy, Survey(sources))
+        planner = RoomPlanner(policy, Survey(sources), Underway(filled=set(spared)))
         with self._state.scenario() as world:
             for pod in waiting if sources else ():
                 if not policy.is_complete:

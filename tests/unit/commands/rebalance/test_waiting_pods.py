@@ -237,7 +237,8 @@ def test_only_the_pods_that_rebalance_leaves_waiting_get_a_drain_or_a_node(cli):
     assert names(driver["rebalance"]["for"]) == [f"late-{number}" for number in range(4)]
     assert [names(drain["for"]) for drain in driver["drains"]] == [[f"late-{n}" for n in range(4, 8)]]
     assert driver["scaleUp"] == {"nodes": 1, "pods": 5}
-    assert "assume that `rebalance` has run" in cli.run("capacity", "-f", cli.file(*objects))[1]
+    text = cli.run("capacity", "-f", cli.file(*objects))[1]
+    assert text.index(" cordon device") < text.index(" rebalance --max-moves") < text.index(" drain device")
 
 
 def test_explain_separates_the_replicas_that_rebalance_serves_from_the_others(cli):

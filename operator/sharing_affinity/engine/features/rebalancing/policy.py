@@ -1,7 +1,9 @@
 """The rules by which ``rebalance`` makes room: for a pending pod, or for a pod that leaves a mixed device."""
 
+from collections.abc import Collection
 from typing import override
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.features.moves.destinations import Arrival, Destinations
 from sharing_affinity.engine.features.moves.movers import Movers
@@ -57,6 +59,6 @@ def drivers_of(state: Handle, scope: Scope) -> set[str]:
     }
 
 
-def on_demand(state: Handle, candidates: Candidates) -> OnDemand:
+def on_demand(state: Handle, candidates: Candidates, cordoned: Collection[DeviceId] = ()) -> OnDemand:
     """Return the planner of the moves for pending pods."""
-    return OnDemand(RebalancePolicy(state, candidates), drivers_of(state, candidates.scope))
+    return OnDemand(RebalancePolicy(state, candidates), drivers_of(state, candidates.scope), cordoned)

@@ -13,13 +13,14 @@ from collections.abc import Collection, Hashable
 from contextlib import suppress
 from functools import partial
 
+from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort, NodeError
 from sharing_affinity.api import Pod
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.moves.rollouts import rolls_on
 from sharing_affinity.engine.features.moves.side_by_side import Move, Relief
 from sharing_affinity.engine.features.room_planner.leaving import take_away_leaving
-from sharing_affinity.engine.features.room_planner.options import TRIALS
+from sharing_affinity.engine.features.room_planner.options import TRIALS, Underway
 from sharing_affinity.engine.features.room_planner.planner import Group, RoomPlanner, may_get_moves
 from sharing_affinity.engine.features.room_planner.policy import Policy
 from sharing_affinity.engine.features.room_planner.survey import Survey, survey_steps
@@ -38,10 +39,11 @@ def survey_of(policy: Policy, drivers: Collection[str]) -> Survey:
 
 
 class OnDemand:
-    """Serves the pending pods by moves off the devices of ``drivers``."""
+    """Serves the pending pods by moves off the devices of ``drivers``. Moves avoid the ``cordoned`` ones."""
 
-    def __init__(self, policy: Policy, drivers: Collection[str]) -> None:
+    def __init__(self, policy: Policy, drivers: Collection[str], cordoned: Collection[DeviceId] = ()) -> None:
         self._state, self._policy, self._drivers, self._now = policy.state, policy, drivers, policy.movers.now
+        self._cordoned = cordoned
         self._placed: set[PodKey] = set()
         """The pending pods that have devices in the caller's simulation."""
 
@@ -78,7 +80,8 @@ class OnDemand:
 
     def _round(self, survey: Survey, world: Scenario, relief: Relief, most: float) -> bool:
         """Go once through the pending pods, and add to ``relief``. Returns whether a pod was served."""
-        planner, before = RoomPlanner(self._policy, survey), len(relief.served)
+        planner = RoomPlanner(self._policy, survey, Underway(closed=set(self._cordoned)))
+        before = len(relief.served)
         for group in self._groups():
             for pod in group.pods:
                 with self._state.scenario() as tried:
