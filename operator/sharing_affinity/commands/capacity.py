@@ -18,6 +18,7 @@ from sharing_affinity.engine import Placed, PodKey
 from sharing_affinity.engine.evaluations import at_once
 from sharing_affinity.engine.features.drains import Drain, Drains, DrainSearch
 from sharing_affinity.engine.features.node_groups.scale_up import ScaleUp
+from sharing_affinity.engine.features.room_planner.urgency import by_urgency
 from sharing_affinity.engine.relocation import loose_among
 from sharing_affinity.engine.reports.capacity import (
     Availability,
@@ -81,7 +82,7 @@ def report(simulation: Simulation, devices: Sequence[DeviceUse], namespace: str 
                 **_served_by_operator(one for one in shortages if one.group.driver == name),
                 **_paused_moves(simulation, (one for one in shortages if one.group.driver == name)),
                 **_cordons([one for one in groups if one.group.driver == name]),
-                **_stays(staying, remedy, [one for one in shortages if one.group.driver == name]),
+                **_stays(simulation, staying, remedy, [one for one in shortages if one.group.driver == name]),
                 **_rebalance(remedy, (pod for driver, pod in refused if driver == name)),
                 "scaleUp": {
                     "nodes": plan.nodes[name],
@@ -148,7 +149,10 @@ def _steps(
         remedy = remedies.best(world) if remedies else None
         if remedy is not None and not remedy.served:
             remedy = None
-        waiting = [pod for pod in waiting if not (remedy and pod.key in remedy.served)]
+        served = remedy.served if remedy else frozenset()
+        # A workload that `rebalance` gives a pod needs no second pod first.
+        waiting = by_urgency(engine.handle, sorted(waiting, key=lambda pod: pod.key not in served))
+        waiting = [pod for pod in waiting if pod.key not in served]
         scale_up = at_once(engine.node_planner.plan(now))
         spared: Collection[DeviceId] = remedy.devices if remedy and spares else ()
         search = DrainSearch(engine.handle, now, repacking=False).run_for(waiting, spared)
@@ -169,11 +173,13 @@ def _paused_moves(simulation: Simulation, shortages: Iterable[Refused]) -> JSON:
     return {"pausedMoves": found} if found else {}
 
 
-def _stays(staying: StayingPods, remedy: Remedy | None, shortages: Sequence[Refused]) -> JSON:
+def _stays(
+    simulation: Simulation, staying: StayingPods, remedy: Remedy | None, shortages: Sequence[Refused]
+) -> JSON:
     """Return the field ``stays``, for the most important groups of pods that the operator does not serve."""
     found: dict[tuple[str, str], JSON] = {}
     firsts = by_importance(by_importance(one.pods)[0] for one in shortages if not one.is_served)
-    for pod in firsts[:_EXPLAINED_GROUPS]:
+    for pod in by_urgency(simulation.engine.handle, firsts)[:_EXPLAINED_GROUPS]:
         for stay in staying.in_the_way(pod.key, remedy if remedy and pod.key in remedy.served else None):
             found.setdefault((stay["namespace"], stay["name"]), stay)
     return {"stays": list(found.values())} if found else {}

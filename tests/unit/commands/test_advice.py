@@ -220,3 +220,40 @@ def test_rebalance_puts_no_pod_on_a_device_that_is_drained_next(cli):
     flags = driver["rebalance"]["command"].split()[2:]
     plan = cli.answer("rebalance", "--dry-run", "-f", cli.file(*objects, rule), *flags, warning="--max-moves")
     assert [pod["name"] for pod in plan["served"]] == ["v"]
+
+
+def behind_a_healthy_workload(objects):
+    """Add two waiting pods: `extra` of the running workload z, and behind it the `only` pod of another."""
+    extra, only = waiter("extra", "one"), waiter("only", "two")
+    running_pod = find(objects, "Pod", "offline-z-0")["metadata"]
+    extra[0]["metadata"] |= {"ownerReferences": running_pod["ownerReferences"]}
+    extra[0]["metadata"]["labels"]["pod-template-hash"] = running.HASH
+    only[0]["metadata"]["ownerReferences"] = [
+        running_pod["ownerReferences"][0] | {"name": "down", "uid": "down"}
+    ]
+    return [*objects, *extra, *only]
+
+
+@pytest.mark.parametrize(("priority", "first"), [(0, "only"), (1, "extra")])
+def test_moves_serve_a_workload_without_a_ready_pod_first_at_equal_priority(cli, priority, first):
+    objects = behind_a_healthy_workload(running.dump("A", "B", "z", keys=[TIER]))
+    find(objects, "Pod", "extra")["spec"]["priority"] = priority
+    assert [pod["name"] for pod in report(cli, *objects)["rebalance"]["for"]] == [first]
+    plan = cli.answer("rebalance", "--dry-run", "-f", cli.file(*objects))
+    assert [pod["name"] for pod in plan["served"]] == [first]
+
+
+@pytest.mark.parametrize(("ready", "first"), [("True", "only"), ("False", "extra")])
+def test_only_drain_serves_a_workload_without_a_ready_pod(cli, ready, first):
+    objects = behind_a_healthy_workload(dump("A", "B", "z", keys=[TIER]))
+    find(objects, "Pod", "offline-z-0")["status"]["conditions"] = [{"type": "Ready", "status": ready}]
+    assert drains(cli, *objects) == {"n0/gpu0": [first]}
+
+
+def test_operator_moves_pods_for_a_workload_without_a_ready_pod_first():
+    objects = behind_a_healthy_workload(running.dump("A", "B", "z", keys=[TIER], policy="Spread"))
+    simulation = of_objects(objects, Options(fence_settle=0.0, move_pods=True), offline.EPOCH)
+    simulation.engine.state.workload_objects.on_demand = False
+    offline.settle(simulation)
+    (driver,) = capacity.report(simulation, ())["drivers"]
+    assert [pod["name"] for pod in driver["servedByOperator"]] == ["only"]

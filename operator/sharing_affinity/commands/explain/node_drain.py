@@ -33,6 +33,7 @@ from sharing_affinity.engine.features.drains import DrainSearch
 from sharing_affinity.engine.features.moves.budgets import Allowance
 from sharing_affinity.engine.features.node_groups.node_holders import is_overhead
 from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.features.room_planner.urgency import by_urgency
 from sharing_affinity.process.command_errors import CommandError, suggestion
 from sharing_affinity.simulator import controller_manager, offline, repacking
 from sharing_affinity.simulator.api_server import budgets
@@ -287,7 +288,7 @@ class _NodeDrain:
             return {"drains": [], "newNodes": []}
         shortages = advice.shortages(self._reports.refused_groups())
         short = by_importance(pod for one in shortages if not one.is_served for pod in one.pods)
-        pods = [pod for pod in short if pod.key in waiting]
+        pods = by_urgency(engine.handle, (pod for pod in short if pod.key in waiting))
         drains = DrainSearch(engine.handle, now, repacking=False).run_for(pods).drains
         plan = at_once(engine.node_planner.plan(now))
         # Pods that wait already would take a part of the new nodes of the same kind.

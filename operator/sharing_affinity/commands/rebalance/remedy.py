@@ -10,12 +10,14 @@ from math import inf
 from typing import Final, NamedTuple
 
 from sharing_affinity.affinity.locks import DeviceId
+from sharing_affinity.api.core.pods import by_importance
 from sharing_affinity.commands.cluster import partial_view
 from sharing_affinity.engine import PodKey
 from sharing_affinity.engine.features.moves.side_by_side import Relief
 from sharing_affinity.engine.features.rebalancing.candidates import Candidates
 from sharing_affinity.engine.features.rebalancing.policy import on_demand
 from sharing_affinity.engine.features.rebalancing.scope import Scope
+from sharing_affinity.engine.features.room_planner.urgency import Urgency, urgencies
 from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.simulator.simulation import Simulation
 
@@ -62,11 +64,16 @@ class Remedies:
         return self._with_empty_dirs if key in self._with_empty_dirs.served else None
 
     def best(self, world: Scenario) -> Remedy:
-        """Return the run that serves the most pods, and simulate its moves for them in ``world``."""
-        best = max(self._plain, self._with_empty_dirs, key=lambda remedy: len(remedy.served))
+        """Return the run that serves the most urgent pods, and simulate its moves for them in ``world``."""
+        best = max(self._plain, self._with_empty_dirs, key=self._worth)
         if best.served:
             self._simulate(world, deletes_empty_dirs=best.deletes_empty_dirs)
         return best
+
+    def _worth(self, remedy: Remedy) -> list[Urgency]:
+        state = self._simulation.engine.handle
+        served = by_importance(state.pods[key] for key in remedy.served)
+        return sorted(urgencies(state, served).values(), reverse=True)
 
     @cached_property
     def _plain(self) -> Remedy:

@@ -5,13 +5,15 @@ finished, so the plan shows which pods are served in the end.
 
 1. A pending pod that fits once the leaving pods are gone takes that room first. It needs no move.
 2. The moves for a pod are kept only if the pod then fits, and if the caller's limit allows all of them.
-3. No pod moves twice. The driver's `allocationPolicy` does not matter.
+3. The most urgent pod gets its moves first (:mod:`urgency`).
+4. No pod moves twice. The driver's `allocationPolicy` does not matter.
 """
 
 from collections import defaultdict
-from collections.abc import Collection, Hashable
+from collections.abc import Collection, Hashable, Iterable
 from contextlib import suppress
 from functools import partial
+from itertools import groupby
 
 from sharing_affinity.affinity.locks import DeviceId
 from sharing_affinity.allocator import Abort, NodeError
@@ -24,6 +26,7 @@ from sharing_affinity.engine.features.room_planner.options import TRIALS, Underw
 from sharing_affinity.engine.features.room_planner.planner import Group, RoomPlanner, may_get_moves
 from sharing_affinity.engine.features.room_planner.policy import Policy
 from sharing_affinity.engine.features.room_planner.survey import Survey, survey_steps
+from sharing_affinity.engine.features.room_planner.urgency import by_urgency
 from sharing_affinity.engine.scenario import Scenario
 from sharing_affinity.engine.types import PodKey
 
@@ -82,13 +85,16 @@ class OnDemand:
         """Go once through the pending pods, and add to ``relief``. Returns whether a pod was served."""
         planner = RoomPlanner(self._policy, survey, Underway(closed=set(self._cordoned)))
         before = len(relief.served)
-        for group in self._groups():
-            for pod in group.pods:
+        groups, refused = self._groups(), set[Hashable]()
+        # Room that needs no move goes by the queue.
+        for group in self._most_urgent_first(groups) if survey.sources else groups:
+            for pod in () if group.like in refused else group.pods:
                 with self._state.scenario() as tried:
                     moves = self._state.evaluations.answer(
                         partial(self._moves_for, planner, group.like, pod, tried)
                     )
                     if moves is None:
+                        refused.add(group.like)
                         break
                     if len(relief.moves) + len(moves) > most:
                         relief.is_cut = True
@@ -117,6 +123,14 @@ class OnDemand:
                 world.keep(outer)
                 return moves
         return None
+
+    def _most_urgent_first(self, groups: Iterable[Group]) -> list[Group]:
+        """Sort the pods of these groups. That splits a group whose pods differ in urgency."""
+        likes = {pod.key: group.like for group in groups for pod in group.pods}
+        # A workload whose pod has got devices here needs no second pod first.
+        pods = by_urgency(self._state, map(self._state.pods.__getitem__, (*sorted(self._placed), *likes)))
+        waiting = (pod for pod in pods if pod.key in likes)
+        return [Group(like, list(equal)) for like, equal in groupby(waiting, lambda pod: likes[pod.key])]
 
     def _groups(self) -> list[Group]:
         """Group the equal pods that still wait for the operator, in the order of the queue."""

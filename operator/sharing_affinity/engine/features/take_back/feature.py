@@ -35,6 +35,7 @@ from sharing_affinity.engine.features.room_planner.leaving import has_left_overs
 from sharing_affinity.engine.features.room_planner.options import Obstacles
 from sharing_affinity.engine.features.room_planner.planner import Group, may_get_moves
 from sharing_affinity.engine.features.room_planner.survey import Survey, survey_steps
+from sharing_affinity.engine.features.room_planner.urgency import urgencies
 from sharing_affinity.engine.features.take_back.emptying import Emptying
 from sharing_affinity.engine.features.take_back.lent_devices import LentDevices
 from sharing_affinity.engine.features.take_back.limits import Limits
@@ -291,7 +292,7 @@ class TakeBack(Feature):
         ]
 
     def _groups(self) -> list[Group]:
-        """List the groups of equal pods that no node has room for, in the order of the queue."""
+        """List the groups of equal pods that no node has room for, the most urgent first."""
         state, groups = self._state, []
         if not self.is_active:
             return []
@@ -300,7 +301,11 @@ class TakeBack(Feature):
                 pods = sorted((state.pods[key] for key in keys), key=_queue_order)
                 if pods and may_get_moves(state, pods[0]):
                     groups.append(Group(state.likeness(pods[0].key), pods))
-        return sorted(groups, key=lambda group: _queue_order(group.pods[0]))
+        groups.sort(key=lambda group: _queue_order(group.pods[0]))
+        if len(groups) > 1:
+            rated = urgencies(state, (pod for group in groups for pod in group.pods))
+            groups.sort(key=lambda group: max(rated[pod.key] for pod in group.pods), reverse=True)
+        return groups
 
     def _going_on(self, groups: Sequence[Group]) -> list[Emptying]:
         """List the emptyings that still serve these groups, and update their waiting pods."""
