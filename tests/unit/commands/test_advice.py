@@ -257,3 +257,22 @@ def test_operator_moves_pods_for_a_workload_without_a_ready_pod_first():
     offline.settle(simulation)
     (driver,) = capacity.report(simulation, ())["drivers"]
     assert [pod["name"] for pod in driver["servedByOperator"]] == ["only"]
+
+
+def what_to_do(cli, *objects):
+    text = cli.run("explain", "pod", "w", "-f", cli.file(*objects))[1].partition("What to do:")[2]
+    return [" ".join(item.split()) for item in text.split("\n  - ")[1:]]
+
+
+def test_explain_names_capacity_before_a_smaller_claim_which_has_a_condition(cli):
+    objects = [*dump("AA", "B", keys=[TIER]), *waiter("w", "online", {"slots": "4"})]
+    assert drains(cli, *objects) == {"n0/gpu1": ["w"]}
+    first, second, *_ = what_to_do(cli, *objects)
+    assert first.startswith("run `sharing-affinity capacity`")
+    assert "only if the pod can work with less, recreate the claim or its template with at most 3" in second
+
+
+@pytest.mark.parametrize(("spec", "is_named"), [({}, True), ({"nodeSelector": {"no": "such"}}, False)])
+def test_explain_names_capacity_only_if_other_pods_are_in_the_way(cli, spec, is_named):
+    advice = what_to_do(cli, *dump("A", "B", keys=[TIER]), *waiter("w", **spec))
+    assert ("sharing-affinity capacity" in advice[-1]) == is_named

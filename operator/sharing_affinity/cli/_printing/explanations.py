@@ -17,6 +17,11 @@ from sharing_affinity.process import tables, terminal
 _SUGGESTIONS: Final = ("hidden", "suggestion")
 _SERVE_AT_ONCE: Final = (Cause.COULD_REPACK.name, Cause.COULD_EVICT.name)
 """The suggestions that were played, and need neither new devices nor waiting."""
+_HELD: Final = (Cause.LOCKED.name, Cause.NO_CAPACITY.name, Cause.IN_USE.name)
+_ASK_CAPACITY: Final = (
+    Actor.ADMINISTRATOR.value,
+    "run `sharing-affinity capacity` to see which drain or new node would serve the pod",
+)
 _HOLDERS: Final = "neverStartedHolders"
 _STUCK: Final = "stuckHolders"
 _DEVICES: Final = 10
@@ -144,6 +149,11 @@ def show(
         if field in content:
             advice = {_with_reason(content[field]): None} | advice
     advice |= {_with_reason(content[field]): None for field in _SUGGESTIONS if field in content}
+    held = (one for one in reasons if one["advice"] and one["actor"] != Actor.OWNER.value)
+    if causes := {one["cause"] for one in held}.intersection(_HELD):
+        # A smaller claim can make the pod crash, so that is never the first advice.
+        is_first = corrections and Cause.NO_CAPACITY.name in causes
+        advice = {_ASK_CAPACITY: None} | advice if is_first else advice | {_ASK_CAPACITY: None}
     if _CORDON in content:
         advice.pop((Actor.ADMINISTRATOR.value, Cause.DEVICE_TAINT.advice), None)
         advice = {_with_reason(content[_CORDON]): None} | advice

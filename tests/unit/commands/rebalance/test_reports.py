@@ -68,6 +68,7 @@ def test_explain_suggests_repacking_before_adding_a_device(cli):
     stateful = dict.fromkeys("AB", "StatefulSet")
     objects = [*dump("A", "B", "cccc", keys=[TIER], kinds=stateful), o.claim("late"), pod]
     _, out, _ = cli.run("explain", "pod", "late", "-f", cli.file(*objects))
-    first, second = out.partition("What to do:\n")[2].splitlines()
+    first, second, third = out.partition("What to do:\n")[2].splitlines()
     assert "--repack" in first
     assert "add a device" in second
+    assert "sharing-affinity capacity" in third

@@ -261,7 +261,7 @@ def _too_full(subject: str, offers: Sequence[_Offer]) -> Iterator[Correction]:
     name, offer = max(short, key=lambda pair: (pair[0], pair[1].free(pair[0])))
     most = _largest(offer.device.capacity[name], free := offer.free(name))
     text = f"{offer.shortage(subject, name)}, available {free}"
-    remedy = f"; to fit, {_RECREATE} at most {most}" if most.nano else ""
+    remedy = f"; only if the pod can work with less, {_RECREATE} at most {most}" if most.nano else ""
     yield Correction(text + remedy, passing=True, has_remedy=bool(remedy))
 
 
