@@ -3,6 +3,7 @@
 ``locks``, ``explain``, ``capacity`` and ``doctor`` share this. The schemas have the fields as ``unusable``.
 """
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
@@ -22,6 +23,13 @@ _TEXTS: Final = {
     Obstacle.OVERLAPPED: "another partition uses its hardware",
 }
 """The obstacles that are no taint of the device."""
+_STATES: Final = {
+    Obstacle.WITHHELD_POOL: "in an unusable pool",
+    Obstacle.UNKNOWN_LOCK: "Unreconstructable or Unknown",
+    Obstacle.DOWN_NODE: "NodeDown",
+    Obstacle.CORDONED_NODE: "NodeCordoned",
+}
+"""The obstacles whose names in JSON and metrics differ from the states that ``locks`` shows."""
 
 
 def fields(use: DeviceUse, users: Iterable[User]) -> JSON:
@@ -54,6 +62,18 @@ def describe(unusable: Mapping[str, Any], *, wide: bool = False) -> str:
 def line(row: Mapping[str, Any], *, wide: bool = False) -> str:
     """Format one of `rows`."""
     return f"device {row['pool']}/{row['device']}: {describe(row, wide=wide)}"
+
+
+def summary(counts: Mapping[str, int], listed: Iterable[Mapping[str, Any]]) -> str:
+    """Format counts by obstacle as ``1 Tainted, 4 NodeCordoned``. ``listed`` are the `rows` of the devices.
+
+    A drain cordons a broken device. That device still counts as tainted, because an uncordon does not help.
+    """
+    found = Counter({Obstacle(reason): count for reason, count in counts.items()})
+    for row in listed:
+        if row["reason"] == Obstacle.CORDONED and any(one["key"] != CORDON.key for one in row["taints"]):
+            found.update({Obstacle.CORDONED: -1, Obstacle.TAINTED: 1})
+    return ", ".join(f"{found[one]} {_STATES.get(one, one)}" for one in Obstacle if found[one])
 
 
 def _taint(taint: Mapping[str, str]) -> str:

@@ -73,6 +73,15 @@ def test_cordon_does_not_hide_the_taint_of_a_driver(cli):
     assert "example.com/lost=79" in tainted[1]
 
 
+def test_capacity_counts_by_the_states_of_locks_but_json_keeps_its_names(cli):
+    objects = [*broken("A", "", ""), cordon("gpu0"), cordon("gpu1")]
+    find(objects, "Node", "n0")["spec"] = {"unschedulable": True}
+    file = cli.file(*objects)
+    said = " ".join(cli.run("capacity", "-f", file)[1].split())
+    assert "3 unusable (1 Cordoned, 1 Tainted, 1 NodeCordoned)" in said
+    assert cli.answer("capacity", "-f", file)["drivers"][0]["unusable"] == {"Cordoned": 2, "CordonedNode": 1}
+
+
 def test_taint_without_effect_is_not_reported(cli):
     objects = broken("A", taint=TAINT | {"effect": "None"})
     assert (states(cli, objects), findings(objects)) == (["Locked"], [])

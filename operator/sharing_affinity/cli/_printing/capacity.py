@@ -77,7 +77,7 @@ def _totals(driver: ReadOnlyJSON) -> Iterator[tuple[str, ...]]:
     devices = {state: driver["devices"][state] for state in ("locked", "clean", "unusable")}
     text = ", ".join(f"{number} {state}" for state, number in devices.items())
     if driver["unusable"]:
-        text += f" ({', '.join(f'{number} {why}' for why, number in driver['unusable'].items())})"
+        text += f" ({unusable_devices.summary(driver['unusable'], driver.get('unusableDevices', ()))})"
     total = sum(devices.values())
     yield "devices", str(total), bar(devices, total), text
     for name, amounts in driver["capacity"].items():
