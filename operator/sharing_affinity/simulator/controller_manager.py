@@ -108,13 +108,13 @@ def _joined(simulation: Simulation, claim: PodKey) -> list[JSON]:
 def stalled(simulation: Simulation) -> Iterator[str]:
     """Warn of the rollouts that could not end."""
     for rollout in simulation.rollouts:
-        yield rollout.plan.workload.describe("", _why_stalled(rollout))
+        yield rollout.plan.workload.describe("", _why_stalled(rollout) + _downtime(rollout))
     for rollout in simulation.applied:
         if rollout.is_over and (rival := _rival(simulation, rollout)):
             why = f"the rollout can stop, because pod {rival} has closed one of its devices, and may get it"
-            yield rollout.plan.workload.describe("", why)
+            yield rollout.plan.workload.describe("", why + _downtime(rollout))
         elif rollout.is_over and rollout.races:
-            yield rollout.plan.workload.describe("", _why_stalled(rollout))
+            yield rollout.plan.workload.describe("", _why_stalled(rollout) + _downtime(rollout))
 
 
 def _rival(simulation: Simulation, rollout: Rollout) -> str:
@@ -129,6 +129,22 @@ def _rival(simulation: Simulation, rollout: Rollout) -> str:
     priority = max((pod.priority for pod in gone), default=0)
     rivals = (plan for plan in plans if simulation.every_pod[plan.pod].priority > priority)
     return next(("/".join(plan.pod) for plan in rivals if used.intersection(plan.devices)), "")
+
+
+def _downtime(rollout: Rollout) -> str:
+    """Say which running replicas a rollout takes down if it stops. The text is empty if it takes none."""
+    plan = rollout.plan
+    had = min(plan.wanted, sum(bool(pod.node_name) for pod in (*plan.current, *plan.old, *plan.surplus)))
+    if rollout.is_over:  # it stops only in another order than the one that was played
+        ends_first = plan.unavailable or any(pod.node_name for pod in plan.surplus)
+        return "; replicas would then be down" if had and plan.replaces and ends_first else ""
+    kept = sum(bool(pod.node_name) for pod in (*plan.current, *rollout.old, *rollout.surging.values()))
+    running = kept + len({*rollout.made} - {*rollout.starting})
+    if running >= had:
+        return ""
+    return (
+        f"; {had - running} running replica(s) would be down" if running else "; the workload would be down"
+    )
 
 
 def _why_stalled(rollout: Rollout) -> str:

@@ -20,6 +20,24 @@ def test_a_rollout_stops_also_after_its_last_old_pod(cli, strategy):
     assert "because 2 new pod(s) stay pending" in dump.errors
 
 
+@pytest.mark.parametrize(
+    ("replicas", "strategy", "ending"),
+    [
+        (1, {"type": "Recreate"}, "stay pending; the workload would be down"),
+        (1, rolling(0, 1), "stay pending; the workload would be down"),
+        (2, rolling(0, 1), "keep their devices; 1 running replica(s) would be down"),
+        (1, rolling(1, 0), "keep their devices"),
+    ],
+)
+def test_a_larger_claim_that_fits_nowhere_says_what_would_be_down(cli, replicas, strategy, ending):
+    dump = Dump(cli, "Deployment", "n1/a", slots=replicas + 1).run("n1/a", replicas).hold("n1/a")
+    dump.objects.append(template("half", o.claim("x", "A", requests=[o.request(slots="2")])["spec"]))
+    manifest = workload("Deployment", "w", "half", replicas=replicas, strategy=strategy)
+    code, _, err = cli.run("simulate", "--fail-on-pending", "-f", dump.file(manifest))
+    (warning,) = (line for line in err.splitlines() if "the rollout stops" in line)
+    assert (code, warning.endswith(ending)) == (1, True), err
+
+
 def test_more_replicas_than_slots_are_no_rollout(cli):
     assert Dump(cli, "Deployment", "n1/a").run("n1/a", 4).apply("a", replicas=6) == ""
 
