@@ -75,3 +75,29 @@ def test_a_terminating_pod_reserves_its_device_until_its_deployment_is_scaled_to
     reservations, locks, explain = shown(site, node)
     assert reservations == []
     assert "is restarting" not in locks + explain
+
+
+@pytest.mark.usefixtures("operator", "starting_pods")
+def test_a_terminating_pod_reserves_the_free_room_only_while_its_deployment_has_a_larger_claim(site):
+    def use(template):
+        claims = [{"name": "nic", "resourceClaimTemplateName": template}]
+        patch = {"spec": {"template": {"spec": {"resourceClaims": claims}}}}
+        path = f"/apis/apps/v1/namespaces/{site.namespace}/deployments/web"
+        site.cluster.request("PATCH", path, patch, content_type=MERGE)
+
+    site.publish(site.node("n1"), ["eth1"])
+    start_deployment(site)
+    site.run("neighbour")
+    site.until_bound("neighbour")
+    create(site, apps.template("larger", site.claim_spec("a", slots=15)))
+    use("larger")
+    site.cluster.request("DELETE", site.path("pod", "web-1-a"))
+    site.until_later_turn()
+
+    site.run("rival")
+    eventually("the operator to refuse the rival", lambda: site.condition_of("rival"))
+    site.until_later_turn()
+    assert not site.node_of("rival")
+
+    use("web")
+    site.until_bound("rival")

@@ -28,6 +28,8 @@ Rules:
 11. A pod for which a device has just been freed goes before the woken pods of its priority (`advance`).
     Older pods that are woken again and again would otherwise take all turns of a busy operator.
 12. Within one priority, the pods of a namespace with a debt come last (:mod:`debts`).
+13. The replacement of a lost replica goes before all other pods of its priority, also before new and advanced
+    ones (`to_front`). Its back-off ends when one of them has its turn.
 
 So the work for an event depends on the number of groups that it may help, not on the number of pending pods.
 """
@@ -48,6 +50,8 @@ from sharing_affinity.engine.types import NotServed, PodKey, Reason, Unplaced
 
 SHARE: Final = 4
 """If new and woken pods wait, each kind gets at least one of this many turns."""
+_FRONT: Final = "!"
+"""Begins the age of a pod in the front of the queue. It sorts before each creationTimestamp."""
 
 type Place = tuple[int, str, PodKey]
 """The sort key of a pod: negative priority, creationTimestamp, namespace and name."""
@@ -115,7 +119,10 @@ class _Group:
     def rank(self) -> Rank | None:
         while self.order and self.members.get(self.order[0][2]) != self.order[0]:
             heapq.heappop(self.order)
-        return (self.order[0][0], not self.advanced, self.order[0]) if self.order else None
+        if not self.order:
+            return None
+        first = self.order[0]
+        return first[0], not (self.advanced or _is_in_front(first)), first
 
     @property
     def lacks_node(self) -> bool:
@@ -195,9 +202,12 @@ class PendingPods:
         self.put(pod)
 
     def to_front(self, pod: Pod) -> None:
-        """Sort a pod before all others of its priority, if it is in the queue."""
+        """Move a queued pod to the front of its priority. The pods there keep their order by age."""
         if pod.key in self._places:
-            self.backdate(pod, "")
+            self.backdate(pod, _FRONT + pod.meta.created)
+
+    def is_in_front(self, key: PodKey) -> bool:
+        return key in self._places and _is_in_front(self._places[key])
 
     def drop(self, key: PodKey) -> None:
         """Remove a pod from the queue, with its last refusal."""
@@ -261,7 +271,7 @@ class PendingPods:
             self._streak = 0
             takes_ready = new is None
         else:
-            prefers_ready = ready.order[0][0] < new[0]
+            prefers_ready = _precedes(ready.order[0], new)
             self._streak = (self._streak + 1) % SHARE
             takes_ready = prefers_ready != (self._streak == 0)
         if takes_ready and ready is not None:
@@ -286,7 +296,12 @@ class PendingPods:
     def _candidates(self, now: float, debt: Debt) -> tuple[Place | None, _Group | None, float]:
         """Return the untried pod and the requeued group that may go next, and the lesser of their debts."""
         self._collect_due(now)
-        new, ready = self._first_new(self._new_order), self._first_ready()
+        new = self._first_new(self._new_order)
+        while new and self._woken_order and _is_in_front(first := self._woken_order[0][0][2]):
+            if not _precedes(first, new):
+                break
+            self._make_ready(heapq.heappop(self._woken_order)[2])
+        ready = self._first_ready()
         if (new is None and ready is None) or now < self._held():
             return None, None, inf
         if not ((new and debt(new[2][0])) or (ready and debt(ready.order[0][2][0]))):
@@ -592,6 +607,15 @@ class PendingPods:
                 self._serial += 1
                 heapq.heappush(self._ready, (rank, self._serial, group))
         return None
+
+
+def _is_in_front(place: Place) -> bool:
+    return place[1].startswith(_FRONT)
+
+
+def _precedes(woken: Place, new: Place) -> bool:
+    """Check whether a woken pod goes before a new one."""
+    return (woken[0], not _is_in_front(woken)) < (new[0], not _is_in_front(new))
 
 
 def _awaits_evaluation(answer: Unplaced | NotServed | None) -> bool:

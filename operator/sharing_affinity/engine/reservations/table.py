@@ -6,7 +6,8 @@
 * A moved workload has shares and room for its replacements, and the part of the lock limit for their way
   back. It admits nobody. The way back outlasts a failed plan.
 * A restarting workload keeps shares or a whole device, its counters, and a part of the lock limit. It admits
-  pods of higher priority, and ends when the workload makes no progress.
+  pods of higher priority, and ends when the workload makes no progress. While it keeps all its replicas
+  running, it also admits the replacement of another workload's lost replica.
 
 A pod that takes devices from unbound pods also reserves these devices, against lower priorities.
 
@@ -48,6 +49,7 @@ class PodView(Protocol):
     table: Table
     pod: Pod
     now: float
+    cache: dict[Hashable, bool]
 
     @property
     def workload(self) -> Ref | None: ...

@@ -58,7 +58,7 @@ class View:
 
     def __init__(self, table: Table, pod: Pod, now: float, overrides: tuple[Override, ...] = ()) -> None:
         self.table, self.pod, self.now, self._overrides = table, pod, now, overrides
-        self._cache: dict[Hashable, bool] = {}
+        self.cache: dict[Hashable, bool] = {}
         self.retry_at: float | None = None
         """When to try the pod again. Set once a reservation that `expires` has blocked the pod."""
 
@@ -69,7 +69,7 @@ class View:
     def _applies(self, reservation: Reservation) -> bool:
         if self.pod.node_name or any(override(reservation) for override in self._overrides):
             return False
-        return reservation.is_active(self.now, self._cache)
+        return reservation.is_active(self.now, self.cache)
 
     def _is_in_the_way(self, reservation: Reservation) -> bool:
         if (applies := self._applies(reservation)) and expires(reservation):

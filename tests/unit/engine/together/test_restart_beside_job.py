@@ -4,6 +4,7 @@ import pytest
 from harness.engine.rollouts import Rolling
 
 from sharing_affinity.engine import durations
+from sharing_affinity.engine.reports.reservations import reserved_devices
 
 NEW = ["web-new0", "web-new1", "web-new2"]
 
@@ -48,11 +49,13 @@ def test_standby_that_saw_the_old_pods_keeps_the_device_reserved_for_their_repla
     assert running(w) == NEW
 
 
-def test_device_goes_to_the_oldest_pending_pod_if_a_job_outlasts_the_restart_reservation():
+def test_lost_replicas_still_go_first_if_a_job_outlasts_the_restart_reservation():
     w = recreated()
+    assert reserved_devices(w.engine.state, w.now)
     w.now += durations.MAX_RESTART_RESERVATION
+    assert not reserved_devices(w.engine.state, w.now)
     w.end("neighbour")
-    assert running(w) == ["rival"]
+    assert running(w) == NEW
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ from harness.engine.rollouts import Rolling, nodes
 
 from sharing_affinity.api.parsing.reader import format_time
 from sharing_affinity.engine import Placed
+from sharing_affinity.engine.reports.reservations import reserved_devices
 
 BOUND = 15 * 60
 
@@ -53,8 +54,8 @@ def test_device_stays_reserved_for_a_while_if_the_claim_of_the_replacement_is_la
     assert [name for name in ("web-1", "rival") if world.devices(name)] == [winner]
 
 
-@pytest.mark.parametrize(("late", "winner"), [(300, "web-1"), (1000, "rival")])
-def test_device_stays_reserved_for_a_while_if_the_operator_has_not_tried_the_replacement(late, winner):
+@pytest.mark.parametrize(("late", "is_reserved"), [(300, True), (1000, False)])
+def test_device_stays_reserved_for_a_while_if_the_operator_has_not_tried_the_replacement(late, is_reserved):
     world = Rolling()
     world.declare("Deployment", replicas=1, strategy={"type": "Recreate"})
     assert world.replica("web-0", "a", slots="4")
@@ -63,8 +64,9 @@ def test_device_stays_reserved_for_a_while_if_the_operator_has_not_tried_the_rep
         world.end("web-0")
         world.replica("web-1", "b")
     world.now += late
+    assert bool(reserved_devices(world.engine.state, world.now)) is is_reserved
     world.wait(2)
-    assert [name for name in ("web-1", "rival") if world.devices(name)] == [winner]
+    assert [name for name in ("web-1", "rival") if world.devices(name)] == ["web-1"]
 
 
 def replaced_beside(*priorities):

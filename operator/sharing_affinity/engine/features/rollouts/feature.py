@@ -19,7 +19,7 @@ from sharing_affinity.engine.workloads.objects import service_of
 
 class Rollouts(Feature):
     def __init__(self, state: Handle) -> None:
-        self._backlog = Backlog(state)
+        self._backlog, self._pending = Backlog(state), state.pending
         self.stalls = Stalls(state)
         self.restarts = Restarts(state, self.stalls.expired)
         self.costs = Costs(state)
@@ -32,6 +32,7 @@ class Rollouts(Feature):
         if self.restarts.by_workload:
             self.restarts.sweep(now)  # a standby has no spare time
         self.restarts.follow(before, pod, now)
+        self.restarts.put_replacements_first(now)
         self.costs.follow(before, pod)
         self.stalls.follow(before, pod, now)
 
@@ -54,6 +55,8 @@ class Rollouts(Feature):
         """
         if (workload := service_of(pod)) is None:
             return self._job_owners.likeness(pod) if self._job_owners.namespaces else None
+        if self._pending.is_in_front(pod.key):
+            return workload, "replaces a lost replica"
         rolls = self.stalls.is_concerned(workload)
         return workload if rolls or workload in self.restarts.by_workload else None
 
@@ -70,6 +73,7 @@ class Rollouts(Feature):
     def spare_time(self, now: float, more: Callable[[], bool]) -> None:
         self._backlog.sort(now)
         self.restarts.sweep(now)
+        self.restarts.put_replacements_first(now)
         self.stalls.review(now, more)
 
     @override

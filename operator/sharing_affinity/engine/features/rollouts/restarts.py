@@ -4,9 +4,12 @@
    that cannot be read is taken to want them, and so is a deleted one that its own controller may create
    again. The victims of preemption reserve nothing, and neither do stuck pods. A device of a node that is
    down is reserved only under a lock limit, of which it keeps a part.
-2. A device on which nothing else runs is reserved whole, because the next pods may have another setting.
+2. A device on which nothing else runs is reserved whole, because the next pods may have another setting. So
+   is the free room of a shared device, while the workload lacks a replica and its next pods request something
+   else than the old pod did.
 3. Only a pod of higher priority may take it. Of several workloads on a device, each keeps its shares, and
-   none may lock it against one of higher priority.
+   none may lock it against one of higher priority. But a Deployment whose rollout takes no replica down
+   reserves nothing against the replacement of a lost replica (rule 7) of equal priority.
 4. The reservation ends soon after the last progress (:mod:`durations`). Progress is a pod of the workload
    that ends or starts, or an ending pod of another workload on the device. So is a starting pod of a workload
    whose old pods have yet to leave the device. It lasts longer while a next pod has had no attempt, or
@@ -14,6 +17,8 @@
 5. A namespace reserves no more devices than its lock limit allows.
 6. The pod of a Job reserves only for another project's controller of that Job, and not after a success. Until
    the Job has been read, its shares are reserved in the name of the Job, for no pod.
+7. For each replica that a workload has lost, one of its waiting pods goes to the front of the queue. The pod
+   stays there after the reservation has ended, so it gets the next room that comes free.
 
 Every replica follows the pods, so a new leader has the same reservations. A new process has only those whose
 pods are still ending (:mod:`backlog`).
@@ -29,7 +34,8 @@ from typing import NamedTuple, override
 
 from sharing_affinity.affinity.locks import DeviceId, Hold
 from sharing_affinity.api import Claim, KeyMap, Pod
-from sharing_affinity.api.apps.controllers import Ref
+from sharing_affinity.api.apps.controllers import Controller, Ref
+from sharing_affinity.api.dra.claim_templates import TEMPLATE
 from sharing_affinity.api.findings import Cause, Finding
 from sharing_affinity.api.parsing.reader import parse_time
 from sharing_affinity.engine import durations
@@ -47,6 +53,8 @@ class Share(NamedTuple):
 
     pod_uid: str
     holds: tuple[Hold, ...]
+    asked: tuple[object, ...]
+    """The requests of each claim of the pod, and the names of their ResourceClaimTemplates."""
 
 
 @dataclass(slots=True)
@@ -58,6 +66,8 @@ class Progress:
     min_ready: int = 0
     awaited: dict[str, float] = field(default_factory=dict)
     """The pods that are ending or starting, by UID, each with the time at which it is overdue."""
+    unreplaced: list[str] = field(default_factory=list)
+    """The UIDs of the pods that have left, less one for each pod that was bound since."""
 
     def note(self, uid: str, overdue: float, now: float) -> None:
         """Record that a pod is ending or starting until the time ``overdue``.
@@ -154,24 +164,76 @@ class KeptDevice(Reservation):
             return bool(controller.replicas) and all(pod.node_name != self._node for pod in served)
         return len(served) < max(controller.replicas, len(live)) or len(set(map(revision_of, live))) > 1
 
+    def _controller(self) -> Controller | None:
+        view = self._state.workload_objects.views.get(self.owner)
+        return view if self.job_pod is None and isinstance(view, Controller) else None
+
+    def lacking(self) -> int:
+        """Count the replicas of the workload that have no devices, or return 0 if it was not read."""
+        if (controller := self._controller()) is None:
+            return 0
+        live = [pod for pod in self._state.workload_objects.pods_of(self.owner) if not pod.meta.deleting]
+        served = sum(map(self._state.is_served, live))
+        if self.owner.kind == "DaemonSet":  # its replicas are not a number
+            return max(len(live) - served, 1)
+        return max(controller.replicas - served, 0)
+
+    def may_lack_replica(self, view: PodView) -> bool:
+        """Check whether the workload lacks a replica, or was not read."""
+        if (key := ("lacks a replica", self.owner)) not in view.cache:
+            view.cache[key] = self._controller() is None or self.lacking() > 0
+        return view.cache[key]
+
+    def _may_need_more(self, view: PodView) -> bool:
+        """Check whether the replacement of a lost replica may need more than the old pod's shares.
+
+        That is also assumed while a read of the workload, or of its ResourceClaimTemplates, is under way.
+        """
+        objects = self._state.workload_objects
+        if self.job_pod is None and objects.controller(self.owner, self.grown_at)[1]:
+            return True
+        if (controller := self._controller()) is None or not self.may_lack_replica(view):
+            return False
+        for name in filter(None, (entry.template for entry in controller.template.claims)):
+            ref = Ref(TEMPLATE, self.owner.namespace, name)
+            if objects.on_demand and objects.ask(ref, self.grown_at):
+                return True
+            asks = made.requests if isinstance(made := objects.views.get(ref), Claim) else name
+            if any(asks not in share.asked for share in self.left.values()):
+                return True
+        return False
+
+    def _gives_way(self, view: PodView) -> bool:
+        """Check whether the pod of ``view`` may use what is reserved for the workload."""
+        if self.priority != view.pod.priority:
+            return self.priority < view.pod.priority
+        if self.owner == view.workload or not self._state.pending.is_in_front(view.pod.key):
+            return False
+        controller = self._controller()
+        only_surges = controller is not None and controller.min_available == controller.replicas
+        return only_surges and not self.may_lack_replica(view)
+
     def _outranks(self, view: PodView) -> bool:
-        return self.owner != view.workload and self.priority >= view.pod.priority
+        return self.owner != view.workload and not self._gives_way(view)
 
     @override
     def closes(self, view: PodView, device: DeviceId, keys: Collection[KeyMap]) -> bool:
         holders = {hold.uid for hold in view.table.ledger.occupancy(device).holds}
         leaving = (one.left for one in _kept_on(view.table, device))
-        if not self._outranks(view) or holders.difference(*leaving):
+        if not self._outranks(view):
             return False
-        if (own := view.own(device)) is None:
+        own, is_shared = view.own(device), bool(holders.difference(*leaving))
+        if not (isinstance(own, KeptDevice) and own.may_lack_replica(view)) and self._may_need_more(view):
             return True
+        if is_shared or own is None:
+            return not is_shared
         has_other_keys = any(hold.keys not in keys for share in self.left.values() for hold in share.holds)
         return own.priority < self.priority and not holders and has_other_keys
 
     @override
     def shares(self, view: PodView, device: DeviceId) -> Sequence[Hold]:
         ledger = view.table.ledger
-        if not (occupancy := ledger.occupancy(device)).holds or self.priority < view.pod.priority:
+        if not (occupancy := ledger.occupancy(device)).holds or self._gives_way(view):
             return ()
         free = [share for uid, share in self._without_victims().items() if not ledger.devices_of(uid)]
         taken = sum(self._is_unbound_successor(hold, view.now) for hold in occupancy.holds)
@@ -203,7 +265,7 @@ class Restarts:
         self._state, self._table, self._expired = state, state.reservations, expired
         self.by_workload: dict[Ref, dict[DeviceId, KeptDevice]] = {}
         self._progress: dict[Ref, Progress] = {}
-        self._swept_at = -inf
+        self._swept_at = self._sorted_at = -inf
         self._unread: dict[Ref, Pod] = {}
         """The unread Jobs in whose name shares are reserved, each with its last pod that has left."""
         self._arrived: dict[PodKey, None] = {}
@@ -231,6 +293,7 @@ class Restarts:
                 startup = 0 if pod.ready else durations.RESTART_POD_STARTUP
                 self._progress[workload].note(pod.meta.uid, now + startup, now)
             if is_new:
+                del self._progress[workload].unreplaced[:1]
                 self._hand_on(pod, workload, now)
 
     def _successor_of(self, pod: Pod, before: Pod | None, now: float) -> Ref | None:
@@ -360,11 +423,15 @@ class Restarts:
                         continue
                     kept = self._reserve(pod, workload, device, now)
                     if claim.meta.uid not in kept.left:
-                        kept.grown_at = now
+                        kept.grown_at, asked = now, _asked_by(pod, (claim, *state.claims_of(pod)))
+                        if pod.meta.uid not in kept.progress.unreplaced:
+                            kept.progress.unreplaced.append(pod.meta.uid)
+                    else:
+                        asked = kept.left[claim.meta.uid].asked
                     if kept.job_pod is None:
                         state.workload_objects.controller(workload, kept.grown_at)  # to be read in time
                     holds = tuple(hold for one, hold in held if one == device)
-                    kept.left[claim.meta.uid] = Share(pod.meta.uid, holds)
+                    kept.left[claim.meta.uid] = Share(pod.meta.uid, holds, asked)
                     kept.left_at = now
                     concerned.update(one.owner for one in _kept_on(self._table, device))
         for owner in concerned & self._progress.keys():
@@ -430,6 +497,23 @@ class Restarts:
         for workload in dict.fromkeys(kept.owner for kept in over):
             self._expired(workload)
         self._trim(now)
+
+    def put_replacements_first(self, now: float) -> None:
+        """Move one waiting pod to the front of the queue for each replica that a workload has lost."""
+        if not self.by_workload or now < self._sorted_at + durations.RESERVATION_RECHECK:
+            return
+        self._sorted_at = now
+        state, pods, pending = self._state, self._state.pods, self._state.pending
+        for own in self.by_workload.values():
+            kept = next(iter(own.values()))
+            if not (waiting := kept.waiting()):
+                continue
+            unbound = (pod for pod in state.workload_objects.pods_of(kept.owner) if not pod.node_name)
+            lost = len(kept.progress.unreplaced) - sum(map(state.is_served, unbound))
+            waiting.sort(key=lambda key: (not pending.is_in_front(key), pods[key].meta.created, key))
+            for key in waiting[: min(max(lost, 0), kept.lacking())]:
+                if not pending.is_in_front(key):
+                    pending.to_front(pods[key])
 
     def _follow_neighbours(self, now: float) -> None:
         """Extend each reservation that is about to expire, if another workload is still to leave its device.
@@ -526,6 +610,10 @@ class Restarts:
 
 def _kept_on(table: Table, device: DeviceId) -> list[KeptDevice]:
     return [one for one in table.by_device.get(device, ()) if isinstance(one, KeptDevice)]
+
+
+def _asked_by(pod: Pod, claims: Iterable[Claim]) -> tuple[object, ...]:
+    return *(claim.requests for claim in claims), *(entry.template for entry in pod.claims)
 
 
 def _ends(pod: Pod) -> bool:
