@@ -55,10 +55,6 @@ def code_of(other: Path | None) -> tuple[str, ...]:
     return ("env", f"PYTHONPATH={other / 'operator'}") if other else ()
 
 
-def has_flag(tree: Path, flag: str) -> bool:
-    return any(flag in file.read_text() for file in tree.glob("operator/sharing_affinity/cli/*.py"))
-
-
 def failed_attempts(cluster: Cluster, prefix: str) -> int:
     """Count how often kube-scheduler has refused the pods whose NAMESPACE/NAME has this prefix."""
     return len(re.findall(rf'"(?:Unable to|Error) schedul.* pod="{prefix}', cluster.logs("scheduler")))
@@ -209,7 +205,7 @@ class Bench:
         """One run in a namespace of its own: pods/s from the first pod made to the last one bound."""
         site = await self.site(name, fenced=kind != "stock")
         await self.use_policies_of(other)
-        named = [f"{SELF_TAINTING}={site.driver}"] if has_flag(other or ROOT, SELF_TAINTING) else []
+        named = [f"{SELF_TAINTING}={site.driver}"]
         with running(self.cluster, self.args, other, named) if kind != "stock" else nullcontext() as operator:
             if webhook := kind == "operator" and not self.args.no_webhook:
                 serve_webhook(self.cluster, operator)

@@ -210,7 +210,7 @@ async def measure(played: Played, stalls: Steps, planners: Steps) -> None:
     # The audit expects the claims of the files.
     played.play([line.replace("ADDED", "DELETED") for line in played.events("first")])
     await until(lambda: played.replayed and not loop.reporting._pools)
-    (status,) = await loop.ask(lambda engine: driver_statuses(state_of(engine), loop.now()))
+    (status,) = await loop.ask(lambda engine: driver_statuses(engine.state, loop.now()))
     gc.collect()
     await others.show(status.name, status.uid, status.generation + 1)
     garbage = gc.collect()
@@ -261,11 +261,6 @@ async def plan_in_vain(played: Played, planners: Steps) -> float:
 def _peak() -> float:
     status = dict(line.split(":", 1) for line in Path("/proc/self/status").read_text().splitlines())
     return int(status["VmHWM"].split()[0]) / 1024
-
-
-def state_of(engine: Any) -> Any:
-    """Return the engine's cluster state, which is private in the checkout of 0.7.0."""
-    return engine.state if hasattr(engine, "state") else engine._state
 
 
 def main(folder: Path) -> None:
