@@ -5,7 +5,8 @@ four devices, and a pod takes a quarter of two distinct ones. So eight pods fit 
 pods coming and going. Here they come in one burst, so a full cluster has room for twice their number.
 
 For each run, all programs start anew on a saved state of etcd. That of kube-scheduler alone has nothing of
-this project. In the other, the driver was adopted under the running pods, and its key has four values.
+this project. The side `policies` adds the installation, but adopts no driver and runs no operator. For the
+other sides, the driver was adopted under the running pods, and its key has four values.
 """
 
 import argparse
@@ -22,15 +23,16 @@ from typing import Final
 
 from harness.control_plane.operator import MERGE, SUBNET, Process, Site, install
 
-from bench._runs import TOGETHER, WHOLE, Bench, Json, running, serve_webhook, until
+from bench._runs import PARAMETER_WRITTEN, TOGETHER, WHOLE, Bench, Json, running, serve_webhook, until
 from e2e.cluster import Cluster
 from sharing_affinity.kube.client import Client
 from sharing_affinity.kube.kinds import CLAIMS
 from sharing_affinity.kube.snapshot import pages
 
 FILLED: Final = ("empty", "half", "full")
-STOCK, WEBHOOK, FAILOVER = "stock", "+webhook", "failover"
-SIDES: Final = ("Pack", "Spread", f"Pack{WEBHOOK}", f"Spread{WEBHOOK}", FAILOVER)
+STOCK, POLICIES, WEBHOOK, FAILOVER = "stock", "policies", "+webhook", "failover"
+WITHOUT_OPERATOR: Final = (STOCK, POLICIES)
+SIDES: Final = ("Pack", "Spread", f"Pack{WEBHOOK}", f"Spread{WEBHOOK}", POLICIES, FAILOVER)
 """The last is Pack with a standby. Its leader is killed after a third of the burst, and not counted."""
 VALUES: Final = 4
 DEVICES, SHARES, COUNT = 4, 4, 2
@@ -69,6 +71,9 @@ class LargeCluster(Bench):
         await self.many(partial(self._add_running, number) for number in range(total))
         await self._save(STOCK)
         install(self.cluster)
+        with running(self.cluster, self.args) as operator:
+            await until("the parameter", partial(operator.said, PARAMETER_WRITTEN), operator)
+        await self._save(POLICIES)
         site.declare(SUBNET)
         with running(self.cluster, self.args) as operator:
             await until("a view of each pool", lambda: len(site.table()) == DEVICES * nodes, operator, 600)
@@ -77,10 +82,11 @@ class LargeCluster(Bench):
 
     async def run(self, side: str) -> dict[str, float]:
         """Measure one burst on a new control plane."""
-        await self._restore(STOCK if side == STOCK else "adopted")
+        has_operator = side not in WITHOUT_OPERATOR
+        await self._restore("adopted" if has_operator else side)
         with ExitStack() as stack:
             operator = standby = None
-            if side != STOCK:
+            if has_operator:
                 spec = {"spec": {"allocationPolicy": "Spread" if side.startswith("Spread") else "Pack"}}
                 self.cluster.request("PATCH", f"{_DRIVERS}/{self._site.driver}", spec, content_type=MERGE)
                 operator = stack.enter_context(running(self.cluster, self.args))
@@ -96,7 +102,7 @@ class LargeCluster(Bench):
                     group.create_task(self._kill_in_burst(operator))
                 figures = await self.measure(self._site, operator, standby)
         claims = [claim async for page in pages(self.admin, CLAIMS) for claim in page["items"]]
-        if found := list(faults(claims, has_key=side != STOCK)):
+        if found := list(faults(claims, has_key=has_operator)):
             raise AssertionError(f"{side}: {', '.join(found)}")
         if side == STOCK:  # all cores work only for the other programs
             figures["limit"] = 1000 * len(os.sched_getaffinity(0)) / (figures[WHOLE] - figures[TOGETHER])

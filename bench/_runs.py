@@ -10,6 +10,7 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
+from datetime import datetime
 from functools import partial
 from itertools import pairwise
 from pathlib import Path
@@ -38,6 +39,8 @@ WHOLE = "whole CPU ms"
 """Also of the API server, etcd and kube-controller-manager."""
 REST, IDLE = 2.0, 0.15
 """A cluster is at rest if it needs less than this share of a core for so many seconds."""
+PARAMETER_WRITTEN = "DeviceClasses with fenced devices"
+"""The operator logs this when it has written the parameter of the policies."""
 SELF_TAINTING = "--self-tainting-drivers"
 DEVICES = [f"eth{number}" for number in range(8)]
 Json = dict[str, Any]
@@ -317,7 +320,7 @@ class Bench:
         await observer.stdout.readline()
         asked = await self.requests()
         spent = self.cpu(standby or operator)
-        started = time.monotonic()
+        started, started_at = time.monotonic(), time.time()
         created = await self.create(starting)
         making = time.monotonic() - started
         try:
@@ -339,11 +342,18 @@ class Bench:
         figures[WHOLE] = (sum(at_rest.values()) - sum(spent.values())) * 1000 / total
         self.last_requests = {what: n / total for what, n in (await self.requests() - asked).most_common()}
         figures["requests"] = sum(self.last_requests.values())
+        figures["creating"] = await self._last_creation(pods) - started_at
         figures[TOGETHER] = figures["scheduler CPU ms"] + figures.get("operator CPU ms", 0)
         figures["attempts"] = 1 + failed_attempts(self.cluster, f"{name}/") / total
         if operator is not None:
             figures["MiB"] = mebibytes(operator)
         return figures
+
+    async def _last_creation(self, path: str) -> float:
+        """Return when the last object was created, within half a second: timestamps have whole seconds."""
+        listed = await self.admin.request("GET", path)
+        last = max(one["metadata"]["creationTimestamp"] for one in listed["items"])
+        return datetime.fromisoformat(last).timestamp() + 0.5
 
     async def at_rest(self, operator: Process | None) -> dict[str, float]:
         """Wait for the Events and views that follow a burst. Returns the CPU time so far."""

@@ -35,8 +35,18 @@ from statistics import median
 from harness.control_plane.operator import install
 
 from bench import _figure as figure
-from bench._large_cluster import FAILOVER, FILLED, PODS, SIDES, STOCK, WEBHOOK, LargeCluster, running_pods
-from bench._runs import REPLICAS, TOGETHER, WHOLE, Bench, checkout, running, show, until
+from bench._large_cluster import (
+    FAILOVER,
+    FILLED,
+    PODS,
+    POLICIES,
+    SIDES,
+    STOCK,
+    WEBHOOK,
+    LargeCluster,
+    running_pods,
+)
+from bench._runs import PARAMETER_WRITTEN, REPLICAS, TOGETHER, WHOLE, Bench, checkout, running, show, until
 from e2e import local, versions
 from e2e.cluster import Cluster
 from e2e.controlplane import FEW_CONTROLLERS
@@ -62,7 +72,7 @@ def main(argv: Sequence[str]) -> int:
     parser.add_argument("--pods", type=int, default=1000)
     parser.add_argument("--nodes", type=int, nargs="+", default=[20], dest="sizes")
     parser.add_argument("--filled", nargs="+", choices=FILLED, help="compare in clusters with running pods")
-    parser.add_argument("--sides", nargs="+", choices=SIDES, default=SIDES[:-1], help="for --filled")
+    parser.add_argument("--sides", nargs="+", choices=SIDES, default=SIDES[:-2], help="for --filled")
     parser.add_argument("--figure", type=Path, help="for --filled: draw pods per second into this SVG file")
     parser.add_argument("--kubernetes", choices=versions.KUBERNETES, default=versions.DEFAULT_MINOR)
     parser.add_argument("--pairs", type=int, default=3, help="runs of each kind; 0 leaves them out")
@@ -188,7 +198,9 @@ async def compare_large(
         medians = {name: median(row[name] for row in rows) for name in rows[0]}
         show(side, medians)
         show("", {what: count for what, count in requests[side].items() if count >= 0.05})
-        rates.setdefault("kube-scheduler alone" if side == STOCK else side, {})[args.nodes] = medians["rate"]
+        if side != POLICIES:
+            name = "kube-scheduler alone" if side == STOCK else side
+            rates.setdefault(name, {})[args.nodes] = medians["rate"]
         if side == STOCK:
             rates.setdefault("limit", {})[args.nodes] = medians["limit"]
         else:
@@ -209,7 +221,8 @@ def judge(nodes: int, filled: str, side: str, runs: Mapping[str, list[dict[str, 
 
     rate, of_limit, cpu, _ = ratio("rate"), ratio("rate", "limit"), ratio(TOGETHER), ratio(WHOLE)
     webhook = side.endswith(WEBHOOK)
-    if filled == "half" and side != FAILOVER and (target := LARGE_TARGETS.get((nodes, webhook))):
+    has_target = filled == "half" and side not in (POLICIES, FAILOVER)
+    if has_target and (target := LARGE_TARGETS.get((nodes, webhook))):
         if rate < target[0] and not (webhook and of_limit >= OF_LIMIT):
             yield "pods per second"
         if cpu > target[1]:
@@ -225,7 +238,7 @@ async def compare(bench: Bench, args: argparse.Namespace) -> list[str]:
         await bench.priority_classes(PRIORITY)
     with running(bench.cluster, args) as first:
         # Until an operator has written the policies' parameter, a write has another cost.
-        await until("the parameter", partial(first.said, "DeviceClasses with fenced devices"), first)
+        await until("the parameter", partial(first.said, PARAMETER_WRITTEN), first)
     for pair in range(args.pairs):
         # The control plane changes with every run, so no kind is always the first.
         for kind in reversed(kinds) if pair % 2 else kinds:

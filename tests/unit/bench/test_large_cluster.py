@@ -35,6 +35,7 @@ def test_faults(values, has_key, found):
     [
         ("Pack", 12.5, 7, []),
         ("Pack", 11, 9, ["pods per second", operator.TOGETHER]),
+        ("policies", 9, 11, []),  # a control has no target
         ("Pack+webhook", 14, 5, []),  # near the limit
         ("Pack+webhook", 13, 7, ["pods per second", operator.TOGETHER]),
     ],
