@@ -97,7 +97,8 @@ KARPENTER = Component("karpenter", GO_MODULES / "karpenter", "1.14.1", rename=((
 # A DRA driver for network interfaces. Start it only through `harness.dranet`, which keeps it off cloud APIs.
 DRANET = Component("dranet", GO_MODULES / "dranet", "1.6.0")
 # Only long tests need Kueue. It does not compile with the libraries of 1.37, so it has those of 1.36.
-KUEUE = Component("kueue", GO_MODULES / "kueue", "0.17.8")
+# The tag leaves out the code of kube-scheduler, which only a feature that is off by default uses.
+KUEUE = Component("kueue", GO_MODULES / "kueue", "0.19.0", tags=("exclude_scheduler_library",))
 # Only long tests need Argo Rollouts. It has the libraries of 1.36, so that it shares Go's cache with them.
 ARGO_ROLLOUTS = Component("argo-rollouts", GO_MODULES / "argo-rollouts", "1.10.0")
 # A program of ours around Flux's library for applying and pruning, for a long test.

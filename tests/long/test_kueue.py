@@ -313,15 +313,11 @@ def test_a_job_for_an_unconverted_resource_holds_quota(batch):
     assert "quota is held" in warnings(batch.cluster)
 
 
-def test_this_version_refuses_claims_with_a_config_or_ignores_claims(batch, kueue):
+def test_a_claim_with_a_config_takes_the_quota_of_its_class(batch):
     template = demo.claim_template("configured", "b")
+    (request,) = template["spec"]["spec"]["devices"]["requests"]
+    request["exactly"]["deviceClassName"] = "nic-a"
     batch.apply(template)
-    configured = {"resourceClaims": [{"name": "nic", "resourceClaimTemplateName": "configured"}], **ON_A}
-    batch.job("refused", "b", **configured)
-    batch.until("refused", "QuotaReserved", "False", "device config is not supported")
-    batch.delete("job/refused")
-
-    kueue.run(featureGates=None)
-    batch.job("uncounted", "b", **configured)
-    assert batch.finished("uncounted") == {("node-a", "eth1", "b")}
-    assert batch.usage("uncounted") == {}
+    batch.job("job", "a", resourceClaims=[{"name": "nic", "resourceClaimTemplateName": "configured"}], **ON_A)
+    assert batch.finished("job") == {("node-a", "eth1", "b")}
+    assert batch.usage("job") == {A: "1"}
