@@ -29,7 +29,8 @@ Rules:
     Older pods that are woken again and again would otherwise take all turns of a busy operator.
 12. Within one priority, the pods of a namespace with a debt come last (:mod:`debts`).
 13. The replacement of a lost replica goes before all other pods of its priority, also before new and advanced
-    ones (`to_front`). Its back-off ends when one of them has its turn.
+    ones (`to_front`). Its back-off ends when one of them has its turn. A replacement that ends an outage goes
+    before the other replacements (`put_first`).
 
 So the work for an event depends on the number of groups that it may help, not on the number of pending pods.
 """
@@ -52,6 +53,8 @@ SHARE: Final = 4
 """If new and woken pods wait, each kind gets at least one of this many turns."""
 _FRONT: Final = "!"
 """Begins the age of a pod in the front of the queue. It sorts before each creationTimestamp."""
+_FIRST: Final = _FRONT * 2
+"""Begins the age of a pod that goes before the others in the front."""
 
 type Place = tuple[int, str, PodKey]
 """The sort key of a pod: negative priority, creationTimestamp, namespace and name."""
@@ -205,6 +208,11 @@ class PendingPods:
         """Move a queued pod to the front of its priority. The pods there keep their order by age."""
         if pod.key in self._places:
             self.backdate(pod, _FRONT + pod.meta.created)
+
+    def put_first(self, pod: Pod) -> None:
+        """Move a queued pod before the others in the front of its priority, unless it is there already."""
+        if pod.key in self._places and not self._places[pod.key][1].startswith(_FIRST):
+            self.backdate(pod, _FIRST + pod.meta.created)
 
     def is_in_front(self, key: PodKey) -> bool:
         return key in self._places and _is_in_front(self._places[key])

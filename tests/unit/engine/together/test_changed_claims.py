@@ -148,3 +148,27 @@ def test_the_older_of_two_lost_replicas_goes_first():
     world.end("filler")
     world.wait(12)
     assert [name for name in ("api-1", "chat-1", "web-1") if world.devices(name)] == ["chat-1"]
+
+
+@pytest.mark.parametrize("shares_the_device", [False, True], ids=["later room", "room that both have left"])
+def test_a_workload_without_replicas_goes_before_an_older_replacement(shares_the_device):
+    """`api` loses one of two replicas, and then `chat` loses its only one. Both need more than before."""
+    world = Rolling(*nodes("n1", "n2"))
+    declare(world, "Deployment", "api", "half", "2", replicas=2, strategy=rolling(0, 1))
+    declare(world, "Deployment", "chat", "half", "2", replicas=1, strategy={"type": "Recreate"})
+    assert world.replica("api-0", "a", node="n1" if shares_the_device else "n2")
+    assert world.replica("api-1", "a", node="n2" if shares_the_device else "n1")
+    assert world.replica("chat-0", "a", node="n1")
+    for name, node, slots in ("neighbour", "n1", "2"), ("filler", "n2", "3"):
+        assert world.start(name, "a", slots=slots, nodeSelector={"kubernetes.io/hostname": node})
+    world.end("api-0")
+    assert not new_pod(world, "api-2")
+    world.wait(2)
+    world.end("chat-0")
+    assert not new_pod(world, "chat-1")
+    world.wait(durations.RESTART_RESERVATION + 12)
+    if not shares_the_device:
+        assert world.start("small", "a", nodeSelector={"kubernetes.io/hostname": "n2"})
+        world.end("filler")
+        world.wait(12)
+    assert [name for name in ("api-2", "chat-1") if world.devices(name)] == ["chat-1"]

@@ -18,7 +18,8 @@
 6. The pod of a Job reserves only for another project's controller of that Job, and not after a success. Until
    the Job has been read, its shares are reserved in the name of the Job, for no pod.
 7. For each replica that a workload has lost, one of its waiting pods goes to the front of the queue. The pod
-   stays there after the reservation has ended, so it gets the next room that comes free.
+   stays there after the reservation has ended, so it gets the next room that comes free. If the workload has
+   no replica left, one of these pods goes before those of workloads that still have one.
 
 Every replica follows the pods, so a new leader has the same reservations. A new process has only those whose
 pods are still ending (:mod:`backlog`).
@@ -511,9 +512,13 @@ class Restarts:
             unbound = (pod for pod in state.workload_objects.pods_of(kept.owner) if not pod.node_name)
             lost = len(kept.progress.unreplaced) - sum(map(state.is_served, unbound))
             waiting.sort(key=lambda key: (not pending.is_in_front(key), pods[key].meta.created, key))
-            for key in waiting[: min(max(lost, 0), kept.lacking())]:
+            replacements = waiting[: min(max(lost, 0), kept.lacking())]
+            for key in replacements:
                 if not pending.is_in_front(key):
                     pending.to_front(pods[key])
+            live = (pod for pod in state.workload_objects.pods_of(kept.owner) if not pod.meta.deleting)
+            if replacements and not any(map(state.is_served, live)):
+                pending.put_first(pods[replacements[0]])
 
     def _follow_neighbours(self, now: float) -> None:
         """Extend each reservation that is about to expire, if another workload is still to leave its device.
