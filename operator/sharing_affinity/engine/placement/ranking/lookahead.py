@@ -5,8 +5,9 @@ places: the least used devices that these pods do not need, and its place with `
 that helps them. So selectors, partitions and CPU need no rule here. Pods of lower priority do not count.
 
 A trial costs as much as a decision. So the pods of a long queue are only counted (:mod:`demand`), and so are
-all pods while many devices are idle. Pods whose selectors or keys are not evaluated yet are counted too.
-Waiting for these would let one namespace hold up another.
+all pods while many devices are idle. Of a long queue, the first pods with several devices are still tried if
+the pod takes an idle device. Pods whose selectors or keys are not evaluated yet are counted too. Waiting for
+these would let one namespace hold up another.
 
 A pod that can be moved later needs no trial, because it cannot keep another pod waiting for long. Counting
 only saves most of those moves.
@@ -68,7 +69,7 @@ class _Lookahead:
     def winner(self) -> Winner:
         attempt, winner, trials = self._attempt, self._first, self._trials
         self._find_refused()
-        if not trials.refused and self._has_many_idle_devices():
+        if not trials.refused and (self._has_many_idle_devices() or self._joins_before_long_queue()):
             return self.winner_by_count()
         self._find_undecided()
         if not (trials.undecided or trials.refused or self._counted):
@@ -97,7 +98,7 @@ class _Lookahead:
         Their need is only counted, and not simulated.
         """
         state, first = self._state, self._first
-        if all(state.ledger.occupancy(one.candidate.id).holds for one in self._chosen):
+        if self._only_joins():
             return first
         others = [key for key in state.pending.undecided() if state.wishes[key] is not self._own]
         demand = IdleDemand(self._attempt, self._competing(others), self._chosen[0])
@@ -105,6 +106,13 @@ class _Lookahead:
             return first
         found = self._trials.place(self._attempt.keeping(demand.needed_devices(first.node, first.solution)))
         return found._replace(spared=rival.key) if found else first
+
+    def _only_joins(self) -> bool:
+        return all(self._state.ledger.occupancy(one.candidate.id).holds for one in self._chosen)
+
+    def _joins_before_long_queue(self) -> bool:
+        others = (key for key in self._state.pending.undecided() if key != self._attempt.pod.key)
+        return self._only_joins() and any(islice(others, _PODS, None))
 
     def _has_many_idle_devices(self) -> bool:
         index = self._state.device_index

@@ -65,6 +65,17 @@ def test_burst_beyond_the_limit_of_extra_devices_is_not_simulated(nodes, pods, m
     assert w.waiting_after_all_turns(names) == []
 
 
+def test_long_queue_is_not_simulated_for_a_pod_that_only_joins_devices_in_use(monkeypatch):
+    w = Gpus(20, 2, (o.SUBNET,))
+    for number in range(20):
+        w.start(subnet="AB"[number % 2], requests=asks(2), nodeSelector={HOST: f"n{number:03}"})
+    trials, after = [], Trials.after
+    monkeypatch.setattr(Trials, "after", lambda *given: trials.append(given) or after(*given))
+    names = [name for value in "AB" * 30 for name in w.queue(1, value, asks(2))]
+    assert w.waiting_after_all_turns(names) == []
+    assert 0 < len(trials) <= 17  # only for the last pods
+
+
 def test_small_pods_leave_the_last_whole_node_to_a_pending_pod_among_many_idle_devices():
     w = Gpus(30, 4)
     for number in range(1, 30):
