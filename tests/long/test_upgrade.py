@@ -175,6 +175,7 @@ def test_upgrade_and_roll_back_with_a_killed_rebalance(cluster, tool, tmp_path):
             until_versions_are(cluster, "new", RELEASE)
         let_pods_get_ready(run)
         run(manual.steps("Undo")[-1])
+        wait_for("the old pod to end", lambda: not {*first} <= {*pods.names()})
 
     assert not history.problem
     assert [fewest_replicas(history, name, 2) for name in tiers] == [1, 1]
